@@ -31,8 +31,10 @@ it.runIf(hasGo() && whyNoQuotas() === null)(
     };
     // With 0.2 of a slow core, compilations and elections take so much that two measurements of the capacity can differ by half.
     const trial = await runTrial(plan, { program, seconds: 15, cores: 0.3 });
-    const seconds = trial.after.map(({ accepted, failed, waiting }) => `${accepted}/${failed}/${waiting}`);
-    const counts = `capacity ${Math.round(trial.capacity)}; then accepted/failed/waiting ${seconds.join(' ')}`;
+    const seconds = trial.after.map(
+      ({ accepted, failed, waiting, speed }) => `${accepted}/${failed}/${waiting}/${speed.toFixed(1)}`,
+    );
+    const counts = `capacity ${Math.round(trial.capacity)}; then accepted/failed/waiting/speed ${seconds.join(' ')}`;
     // A pause of the machine can cause an election too. The model and the long tier count them.
     expect(judge({ ...trial, elections: 0 }), counts).toEqual([]);
   },

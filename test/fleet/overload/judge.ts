@@ -33,8 +33,8 @@ export interface Judged {
 
 /** Returns the number of seconds until nearly all calls succeeded and few waited; null if that did not happen. */
 export function recoverySeconds({ capacity, after }: Pick<Trial, 'capacity' | 'after'>): number | null {
-  const isWell = ({ accepted, failed, waiting }: Span): boolean =>
-    failed < accepted / 20 && waiting < capacity;
+  const isWell = ({ accepted, failed, waiting, speed }: Span): boolean =>
+    failed < accepted / 20 && waiting < capacity * speed;
   const at = after.findIndex(
     (_, i) => after.slice(i, i + STEADY_SECONDS).filter(isWell).length === STEADY_SECONDS,
   );
@@ -45,8 +45,8 @@ export function needsMoreSeconds(trial: Pick<Trial, 'capacity' | 'after'>): bool
   return trial.after.length < RECOVERY_SECONDS_MAX + STEADY_SECONDS && recoverySeconds(trial) === null;
 }
 
-export function goodput({ capacity }: Pick<Trial, 'capacity'>, { done, seconds }: Span): number {
-  return done / seconds / capacity;
+export function goodput({ capacity }: Pick<Trial, 'capacity'>, { done, seconds, speed }: Span): number {
+  return done / seconds / (capacity * speed);
 }
 
 /** Returns the violated rules, for people. */

@@ -9,6 +9,7 @@ import { until, WAIT_MS } from '../../support/real-cluster.js';
 import { ROOT } from '../../support/root.js';
 import type { Addresses } from '../processes.js';
 import type { Shape } from './plan.js';
+import { Speedometer } from './speed.js';
 
 export const NO_COUNTS = {
   /** Submissions that have begun, those that were confirmed, and the attempts that failed. */
@@ -32,11 +33,13 @@ export type Counts = typeof NO_COUNTS;
 export interface Span extends Counts {
   readonly seconds: number;
   readonly waiting: number;
+  /** The speed of the cores, as a multiple of that during the measurement of the capacity. */
+  readonly speed: number;
 }
 
-export function spanOf(before: Counts, after: Counts, seconds: number): Span {
+export function spanOf(before: Counts, after: Counts, seconds: number, speed = 1): Span {
   const changes = Object.entries(after).map(([name, count]) => [name, count - before[name as keyof Counts]]);
-  return { ...Object.fromEntries(changes), seconds, waiting: after.offered - after.accepted };
+  return { ...Object.fromEntries(changes), seconds, speed, waiting: after.offered - after.accepted };
 }
 
 export interface Target {
@@ -69,7 +72,12 @@ export class Load {
   readonly #closed: Promise<unknown>;
   readonly #weight = new CpuQuota();
   readonly #onSecond: (span: Span) => void;
-  #waitingMax: number;
+  readonly #waitingMax: number;
+  readonly #speedometer = new Speedometer();
+  /** Jobs per second, and the reading of the speedometer at which they completed. Null until they are measured. */
+  #capacity: { readonly rate: number; readonly reading: number } | null = null;
+  /** `Span.speed` of the latest second. */
+  #speed = 1;
 
   constructor(program: string, shape: Shape, target: Target, onSecond: (span: Span) => void = () => {}) {
     const isStream = shape.edge === 'sdk' || shape.edge === 'rabbitmq';
@@ -85,11 +93,20 @@ export class Load {
     });
   }
 
-  /** Offers jobs at this rate from now on, and resolves after `seconds`. */
+  /**
+   * Offers jobs at this rate from now on, and resolves after `seconds`. The rate follows the speed of the cores, so that it stays the same
+   * share of the capacity.
+   */
   offer(rate: number, seconds: number): Promise<Span> {
-    this.#child.stdin!.write(`${Math.round(rate)} ${this.#waitingMax}\n`);
     return this.#measure(async () => {
-      for (let i = 0; i < seconds; i++) this.#onSecond(await this.#measure(() => sleep(1_000)));
+      for (let i = 0; i < seconds; i++) {
+        const capacity = (this.#capacity?.rate ?? Infinity) * this.#speed;
+        const waitingMax = Math.min(this.#waitingMax, Math.round(WAITING_SECONDS * capacity));
+        this.#child.stdin!.write(`${Math.round(rate * this.#speed)} ${waitingMax}\n`);
+        const second = await this.#measure(() => sleep(1_000));
+        this.#speed = second.speed;
+        this.#onSecond(second);
+      }
     });
   }
 
@@ -100,13 +117,15 @@ export class Load {
     await this.offer(CLOSED, 7);
     for (const quota of quotas) quota.limit(cores);
     await this.offer(CLOSED, 2);
+    const read = this.#speedometer.start();
     // Shorter periods differ by a quarter, with the number of collections and compilations in them.
     const { done, seconds } = await this.offer(CLOSED, 12);
-    this.#waitingMax = Math.min(this.#waitingMax, Math.round((WAITING_SECONDS * done) / seconds));
-    return done / seconds;
+    this.#capacity = { rate: done / seconds, reading: read() };
+    return this.#capacity.rate;
   }
 
   async kill(): Promise<void> {
+    this.#speedometer.stop();
     this.#child.kill('SIGKILL');
     await this.#closed;
     // The workers in Java end a moment later.
@@ -115,9 +134,10 @@ export class Load {
   }
 
   async #measure(wait: () => Promise<unknown>): Promise<Span> {
-    const [before, fromMs] = [this.counts, performance.now()];
+    const [before, fromMs, read] = [this.counts, performance.now(), this.#speedometer.start()];
     await wait();
     if (this.#child.exitCode !== null) throw new Error(`the load has ended with ${this.#child.exitCode}`);
-    return spanOf(before, this.counts, (performance.now() - fromMs) / 1_000);
+    const speed = this.#capacity === null ? 1 : read() / this.#capacity.reading;
+    return spanOf(before, this.counts, (performance.now() - fromMs) / 1_000, speed);
   }
 }

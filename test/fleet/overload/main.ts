@@ -71,10 +71,10 @@ const { seed, seeds, seconds, cores, edge, nodesOf, curve, model, logs, verbose,
     }
   >();
 
-function printSecond({ seconds: _, ...counts }: Span): void {
+function printSecond({ seconds: _, speed, ...counts }: Span): void {
   if (verbose)
     console.log(
-      `    ${Object.entries(counts)
+      `    speed ${speed.toFixed(2)}, ${Object.entries(counts)
         .flatMap(([name, value]) => (value ? `${name} ${value}` : []))
         .join(', ')}`,
     );

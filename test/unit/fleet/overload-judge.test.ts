@@ -3,7 +3,7 @@ import { judge, type Trial } from '../../fleet/overload/judge.js';
 import { NO_COUNTS, type Span } from '../../fleet/overload/load.js';
 import { drawPlan, EDGES, TRIGGERS } from '../../fleet/overload/plan.js';
 
-const span = (counts: Partial<Span>): Span => ({ ...NO_COUNTS, seconds: 1, waiting: 0, ...counts });
+const span = (counts: Partial<Span>): Span => ({ ...NO_COUNTS, seconds: 1, waiting: 0, speed: 1, ...counts });
 const well = span({ accepted: 65 });
 const after = (seconds: number, ill: Partial<Span>) => [...Array(seconds).fill(span(ill)), well, well, well];
 const passing: Trial = {
@@ -20,9 +20,12 @@ const passing: Trial = {
 it.each<[Partial<Trial>, string | null]>([
   [{}, null],
   [{ burst: span({ done: 49 }) }, 'only 0.49'],
+  [{ burst: span({ done: 98, speed: 2 }) }, 'only 0.49'],
+  [{ burst: span({ done: 25, speed: 0.5 }) }, null],
   [{ burst: span({ done: 50, bystanderFailed: 1 }) }, 'bystander'],
   [{ after: after(31, { accepted: 65, failed: 10 }) }, 'within 30 s'],
   [{ after: after(31, { accepted: 65, waiting: 100 }) }, 'within 30 s'],
+  [{ after: after(31, { accepted: 65, waiting: 50, speed: 0.5 }) }, 'within 30 s'],
   [{ after: after(31, {}) }, 'within 30 s'],
   [{ total: span({ aborted: 1 }) }, 'aborted'],
   [{ total: span({ repeated: 1 }) }, 'started again'],
