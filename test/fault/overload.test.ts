@@ -29,8 +29,8 @@ it.runIf(hasGo() && whyNoQuotas() === null)(
       library: 'usual',
       memoryBytes: 2 * 2 ** 30,
     };
-    // With 0.2 of a slow core, compilations and elections take so much that two measurements of the capacity can differ by half.
-    const trial = await runTrial(plan, { program, seconds: 15, cores: 0.3 });
+    // With 0.3 of a slow core, a call takes half of its deadline without any overload, and a recovery takes from 3 to 27 s.
+    const trial = await runTrial(plan, { program, seconds: 15, cores: 0.4 });
     const seconds = trial.after.map(
       ({ accepted, failed, waiting, speed }) => `${accepted}/${failed}/${waiting}/${speed.toFixed(1)}`,
     );
