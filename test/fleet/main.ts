@@ -1,6 +1,6 @@
 /** `npm run fleet`: runs fleets of workers through rollouts and faults, and judges them. docs/internals/reliability.md describes it. */
 
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Command, Option } from 'commander';
@@ -36,7 +36,7 @@ const options = new Command('npm run fleet --')
   )
   .option('--clients <n>', 'clients in each cell of that table', count, 100)
   .addOption(new Option('--mode <mode>', 'only such clients').choices(MODES))
-  .option('--logs <folder>', 'keeps the logs of the nodes there')
+  .option('--logs <folder>', 'keeps the logs of the nodes and the events of the jobs there')
   .parse()
   .opts<{
     seed: number;
@@ -93,6 +93,12 @@ async function runAll(directory: string): Promise<number> {
     console.log(`seed ${seed}: ${mix}; ${plan.route}; ${Math.round(100 * plan.busyShare)} % busy`);
     const logs = options.logs && join(options.logs, `${seed}`);
     const run = await Fleet.run(plan, { program, server, logs, jobMsMax: workers >= LARGE ? 20_000 : 2_000 });
+    if (logs) {
+      const lines = run.jobs.map(({ atMs, ...event }) =>
+        JSON.stringify({ time: new Date(performance.timeOrigin + atMs), ...event }),
+      );
+      writeFileSync(join(logs, 'jobs.log'), `${lines.join('\n')}\n`);
+    }
     printFigures(run);
     const problems = judge(run);
     for (const problem of problems) console.log(`  FAILED: ${problem}`);
