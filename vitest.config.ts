@@ -157,11 +157,8 @@ const SMALL_LOG = { GEARMESH_SEGMENT_BYTES: '8MiB' };
 /** Settings of nodes in tests that are not about failover. A busy machine then causes no election, and idle nodes cost less. */
 const CALM = { GEARMESH_ELECTION_TIMEOUT_MS: '1500', GEARMESH_HEARTBEAT_MS: '200' };
 
-/** For clusters with the default timeouts that share the cores with other tests, and so starve each other. */
+/** For clusters that share the cores with other tests. A starved node would count as sick, and send its clients away. */
 const CROWDED = { GEARMESH_NODE_SICK_MS: '0' };
-
-/** Projects whose browsers and commands can starve a node, and in which no test needs the detection of that. */
-const STARVING = ['browser', 'agent'];
 
 /** Prints only the tests that fail. A terminal also shows the progress. */
 class ShortReporter extends DefaultReporter {
@@ -200,7 +197,7 @@ export default defineConfig(({ mode }) => {
         ...['integration', 'browser', 'examples', 'compat', 'agent'].map((name) =>
           project(name, 3, below(name), {
             ...PROCESSES,
-            env: { ...CALM, ...SMALL_LOG, ...(STARVING.includes(name) && CROWDED) },
+            env: { ...CALM, ...SMALL_LOG, ...CROWDED },
           }),
         ),
         project('install', 3, INSTALL, { ...PROCESSES, env: SMALL_LOG }),

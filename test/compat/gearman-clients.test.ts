@@ -2,7 +2,7 @@ import type { ChildProcess } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { Worker } from '../../src/sdk/worker/index.js';
-import { KEEP_PORT_OPEN, RawGearman } from '../support/gearman.js';
+import { RawGearman } from '../support/gearman.js';
 import { type GearmanClient, gearmanClients } from '../support/gearman-clients.js';
 import { type Done, RUN_MS, run, start, stopAll, TOOLS, title } from '../support/gearman-programs.js';
 import { RealCluster, until } from '../support/real-cluster.js';
@@ -18,7 +18,7 @@ const perl = CLIENTS.find(({ name }) => name.startsWith('Perl'))!;
 let cluster: RealCluster;
 
 beforeAll(async () => {
-  cluster = await RealCluster.start({ flags: KEEP_PORT_OPEN });
+  cluster = await RealCluster.start();
 });
 
 afterEach(stopAll);

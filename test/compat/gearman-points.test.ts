@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { PACKET_TYPE, packet, REQUEST_MAGIC, RESPONSE_MAGIC } from '../../src/server/api/gearman/packets.js';
-import { argsOf, KEEP_PORT_OPEN, RawGearman } from '../support/gearman.js';
+import { argsOf, RawGearman } from '../support/gearman.js';
 import { RealCluster, until, WAIT_MS } from '../support/real-cluster.js';
 import { resetSocket } from '../support/reset-socket.js';
 
@@ -15,7 +15,7 @@ let opened: RawGearman[] = [];
 const RETRIES = 2;
 
 beforeAll(async () => {
-  cluster = await RealCluster.start({ flags: [...KEEP_PORT_OPEN, '--gearman-job-retries', String(RETRIES)] });
+  cluster = await RealCluster.start({ flags: ['--gearman-job-retries', String(RETRIES)] });
 });
 
 afterEach(() => {

@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import type { Client } from '../../src/sdk/client/index.js';
 import { gearmesh } from '../support/cli.js';
-import { KEEP_PORT_OPEN, RawGearman } from '../support/gearman.js';
+import { RawGearman } from '../support/gearman.js';
 import { RealCluster, type RealNode } from '../support/real-cluster.js';
 
 /**
@@ -18,7 +18,7 @@ let client: Client;
 let opened: RawGearman[] = [];
 
 beforeAll(async () => {
-  cluster = await RealCluster.start({ flags: KEEP_PORT_OPEN });
+  cluster = await RealCluster.start();
   client = cluster.client();
 });
 

@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { portError } from '../../src/tools/cli/dev/dev-ports.js';
-import { KEEP_PORT_OPEN, RawGearman } from '../support/gearman.js';
+import { RawGearman } from '../support/gearman.js';
 import { debianClients } from '../support/gearman-clients.js';
 import { RealCluster, until } from '../support/real-cluster.js';
 import { ROOT } from '../support/root.js';
@@ -24,7 +24,7 @@ let cluster: RealCluster;
 let running: ChildProcess[] = [];
 
 beforeAll(async () => {
-  if (missing === '') cluster = await RealCluster.start({ gearmanPort: PORT, flags: KEEP_PORT_OPEN });
+  if (missing === '') cluster = await RealCluster.start({ gearmanPort: PORT });
 });
 
 afterEach(async () => {

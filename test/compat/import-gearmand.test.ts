@@ -5,7 +5,7 @@ import { once } from 'node:events';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { Worker } from '../../src/sdk/worker/index.js';
 import { CliProcess, gearmesh } from '../support/cli.js';
-import { KEEP_PORT_OPEN, RawGearman } from '../support/gearman.js';
+import { RawGearman } from '../support/gearman.js';
 import { gearmanTools } from '../support/gearman-clients.js';
 import { Gearmand, gearmandMissing } from '../support/gearmand.js';
 import { RealCluster, until } from '../support/real-cluster.js';
@@ -23,7 +23,7 @@ let cluster: RealCluster;
 let gearmand: Gearmand;
 
 beforeAll(async () => {
-  if (missing === '') cluster = await RealCluster.start({ flags: KEEP_PORT_OPEN });
+  if (missing === '') cluster = await RealCluster.start();
 });
 
 beforeEach(async () => {

@@ -8,7 +8,6 @@ import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { parse } from 'yaml';
 import { gearmesh } from '../support/cli.js';
-import { KEEP_PORT_OPEN } from '../support/gearman.js';
 import { debianClients } from '../support/gearman-clients.js';
 import { RUN_MS } from '../support/gearman-programs.js';
 import { RealCluster } from '../support/real-cluster.js';
@@ -34,7 +33,7 @@ it.skipIf(NO_PHP || lacksProgram('supervisord'))(
   async () => {
     const { 'listen-gearman': _, ...settings } = parse(codeBlocks(PAGE, 'yaml')[0]!);
     const flags = Object.entries(settings).map(([name, value]) => `--${name}=${value}`);
-    const secure = await SecureCluster.start({ nodes: 3, flags: [...flags, ...KEEP_PORT_OPEN] });
+    const secure = await SecureCluster.start({ nodes: 3, flags });
     const folder = mkdtempSync(join(tmpdir(), 'gearmesh-pecl-'));
     onTestFinished(async () => {
       await secure.remove();

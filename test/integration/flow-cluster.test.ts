@@ -3,7 +3,7 @@ import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import type { Client } from '../../src/sdk/client/index.js';
 import { Worker } from '../../src/sdk/worker/index.js';
 import { Gate } from '../support/gate.js';
-import { KEEP_PORT_OPEN, RawGearman } from '../support/gearman.js';
+import { RawGearman } from '../support/gearman.js';
 import { submitMany } from '../support/jobs.js';
 import { PlainHttp } from '../support/plain-http.js';
 import { RealCluster, until } from '../support/real-cluster.js';
@@ -17,7 +17,7 @@ let cluster: RealCluster;
 let client: Client;
 
 beforeAll(async () => {
-  cluster = await RealCluster.start({ flags: KEEP_PORT_OPEN });
+  cluster = await RealCluster.start();
   client = cluster.client();
   // A lost lease would free its slot while its handler still runs.
   await client.cluster.changeSettings({ sessionGraceMs: WAIT_MS, ackTimeoutMs: WAIT_MS });

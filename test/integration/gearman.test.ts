@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import type { Client, JobInfo, RunEvent } from '../../src/sdk/client/index.js';
-import { argsOf, KEEP_PORT_OPEN, RawGearman, type ReceivedPacket } from '../support/gearman.js';
+import { argsOf, RawGearman, type ReceivedPacket } from '../support/gearman.js';
 import { RealCluster } from '../support/real-cluster.js';
 
 /** Goal: Gearman clients and workers observe the same behaviour as with gearmand. */
@@ -9,7 +9,7 @@ let cluster: RealCluster;
 let opened: RawGearman[] = [];
 
 beforeAll(async () => {
-  cluster = await RealCluster.start({ flags: KEEP_PORT_OPEN });
+  cluster = await RealCluster.start();
 });
 
 afterEach(() => {

@@ -12,9 +12,6 @@ import {
 
 const WAIT_MS = 60_000;
 
-/** Flags for a cluster that shares the cores with other tests. A node that they starve would count as sick, and close its port. */
-export const KEEP_PORT_OPEN = ['--node-sick-ms', '0'] as const;
-
 type Name = keyof typeof PACKET_TYPE;
 
 export interface ReceivedPacket {

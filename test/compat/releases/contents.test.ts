@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterEach, describe, expect, it, vi } from 'vitest';
+import { afterEach, describe, expect, it } from 'vitest';
 import { findDivergence, type RealCluster } from '../../support/real-cluster.js';
 import { differences, readContents } from '../../support/releases/contents.js';
 import {
@@ -13,9 +13,6 @@ import {
   releases,
   sampled,
 } from '../../support/releases/recorded.js';
-
-// Each node is read by its own address, so a busy machine must not make it send its clients to the others.
-vi.stubEnv('GEARMESH_NODE_SICK_MS', '0');
 
 /**
  * Goal: an upgrade loses no data. The current program opens each recorded data directory. Its API returns the same
