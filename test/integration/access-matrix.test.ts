@@ -50,8 +50,11 @@ const subjects = new Map<string, Subject>();
 let targets = 0;
 
 beforeAll(async () => {
-  // A node with longer timeouts does not offer WatchFitness.
-  secure = await SecureCluster.start({ nodes: 1, flags: ['--election-timeout-ms', '1000'] });
+  // A node does not offer WatchFitness with longer timeouts, or without the detection of sickness.
+  secure = await SecureCluster.start({
+    nodes: 1,
+    flags: ['--election-timeout-ms', '1000', '--node-sick-ms', '600'],
+  });
   const add = (name: string, role: Subject['role'], token?: string, hasAllFunctions = false): GrpcCaller => {
     const caller = new GrpcCaller(secure.cluster.endpoints[0]!, secure.tls);
     caller.token = token;
