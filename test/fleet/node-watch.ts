@@ -9,6 +9,8 @@ import type { RealNode } from '../support/real-cluster.js';
 const PROBE_MS = 5_000;
 const SCRAPE_MS = 10_000;
 const PAUSE_MS = 1_000;
+/** Prometheus has its own host, and so its own turns for handshakes. In the queue of the fleet's host, a paced node would drop some. */
+const PROMETHEUS_HOST = '127.0.0.4';
 
 /** Watches one node as Kubernetes and Prometheus do, but more often. */
 export class NodeWatch {
@@ -23,7 +25,7 @@ export class NodeWatch {
   #isExcused = false;
   #excuses = 0;
   #scraped = { pid: 0, connections: 0 };
-  readonly #agent = new Agent({ keepAlive: true });
+  readonly #agent = new Agent({ keepAlive: true, localAddress: PROMETHEUS_HOST });
   readonly #stop = new AbortController();
 
   constructor(node: RealNode, { scrapes = true } = {}) {
